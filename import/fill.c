@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: GPL-2.0-or-later */
 #include "import/fill.h"
 
+#include "base/crc32c.h"
 #include "base/file.h"
 #include "base/scope.h"
 #include "hypervisor/host/disk_format.h"
@@ -9,6 +10,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #define DISK_ALIGNMENT 4096
@@ -163,10 +165,24 @@ fill_compare(const struct fill *fill)
             return errno == ENOENT ? -EILSEQ : WHY_ERRNO(&job->why, path);
 
         int error = image_compare(job, &medium->image, path, &same);
+        if (!error && !same)
+            error = check_idle(fill, fill->media, fill->count);
         if (error || !same)
             return error ? error : -EILSEQ;
     }
     return check_idle(fill, fill->media, fill->count);
+}
+
+uint32_t
+fill_chains_sum(const struct fill *fill)
+{
+    json_auto_t *chains = json_array();
+    for (size_t n = 0; n < fill->count; n++)
+        if (fill->media[n].is_disk)
+            json_array_append_new(chains, image_chain(&fill->media[n].image));
+
+    CLEANUP_FREE char *text = json_dumps(chains, JSON_COMPACT | JSON_SORT_KEYS);
+    return text ? crc32c(text, strlen(text)) : 0;
 }
 
 int

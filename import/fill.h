@@ -35,5 +35,7 @@ int fill_prepare(struct fill *fill) BOT_CHECK_RESULT;
 int fill_run(struct fill *fill) BOT_CHECK_RESULT;
 /* Compares them with the files in the folder instead.  -EILSEQ, without a message: they differ. */
 int fill_compare(const struct fill *fill) BOT_CHECK_RESULT;
+/* Returns a checksum of the chains of its open disks (image_chain()). */
+uint32_t fill_chains_sum(const struct fill *fill);
 
 #endif

@@ -8,6 +8,7 @@
 
 #include "api/args.h"
 #include "base/conf.h"
+#include "base/crc32c.h"
 #include "base/file.h"
 #include "base/room.h"
 #include "base/rpc.h"
@@ -139,6 +140,18 @@ define(const struct import *import, struct guest *guest, bool is_final)
     return error ? error : check_uuid(import, guest);
 }
 
+static const char *
+identity_of(const json_t *machine)
+{
+    return json_str(machine, *json_str(machine, "uuid") ? "uuid" : "name");
+}
+
+static uint32_t
+identity_sum(const json_t *machine)
+{
+    return crc32c(identity_of(machine), strlen(identity_of(machine)));
+}
+
 static int
 open_warm(const struct import *import, struct guest *guest)
 {
@@ -154,14 +167,13 @@ open_warm(const struct import *import, struct guest *guest)
                        "%s is an independent or shared disk, which a snapshot does not freeze: "
                        "change its mode in VMware, or use a cold import",
                        json_str(disk, "address"));
-    const char *source = json_str(machine, *json_str(machine, "uuid") ? "uuid" : "name");
-    int error = warm_open(import->volume, guest->fill.name, source, warm, why);
+    int error = warm_open(import->volume, guest->fill.name, identity_of(machine), warm, why);
     if (error)
         return error;
     if (import->is_cutover && !warm->exists)
         return WHY(why, -ENOENT,
                    "there is no warm copy of %s on this volume: run --warm first, with the same "
-                   "--name and --volume",
+                   "--name and --volume.  If it was imported and renamed, give its new --name",
                    guest->fill.name);
     if (import->is_warm)
         machine_drop_note(machine, VMX_NOTE_UNCLEAN);
@@ -389,6 +401,15 @@ static int
 write_mark(const struct import *import, const struct guest *guest)
 {
     const char *mark = import->job->args.mark;
+    char encoded[BASELINE_MARK_SIZE];
+    if (!mark && import->is_cutover) {
+        const struct baseline_origin origin = {
+            .machine = identity_sum(guest->fill.machine),
+            .disks = fill_chains_sum(&guest->fill),
+            .stays_off = import->job->args.virtio && !guest->has_virtio_disks,
+        };
+        mark = baseline_encode(&origin, encoded);
+    }
     if (!mark)
         return 0;
 
@@ -571,28 +592,122 @@ find_baseline(const struct import *import, const char *name, char ret_folder[PAT
     return !text_check_name(name) && baseline_find(ret_folder, ret_baseline);
 }
 
-/* Reports the guest if an earlier cutover has published it, and only its comparison is left. */
-static bool
-continue_cutover(const struct import *import, const json_t *machine)
+/* A guest that is imported already, with its source. */
+struct examination {
+    json_t *machine;
+    const char *name, *folder;
+    const struct baseline_origin *origin; /* may be NULL */
+};
+
+/* Opens the source's disks for 'examine'. */
+static int
+with_media(const struct import *import, const struct examination *it,
+           int (*examine)(struct fill *, const struct baseline_origin *))
 {
-    char own[GUEST_NAME_SIZE], folder[PATH_MAX], path[PATH_MAX];
-    const char *name = name_for(import, machine, own);
+    CLEANUP_FREE struct guest *guest = calloc(1, sizeof *guest);
+    if (!guest)
+        return WHY(&import->job->why, -ENOMEM, "out of memory");
+    if (json_array_size(json_object_get(it->machine, "disks")) > GUEST_DISKS_MAX)
+        return -EILSEQ;
+
+    struct fill *fill = &guest->fill;
+    fill->job = import->job;
+    fill->source = &import->source;
+    fill->machine = it->machine;
+    text_copy(fill->name, it->name);
+    text_copy(fill->folder, it->folder);
+
+    int error = open_media(import, guest);
+    if (!error)
+        error = examine(fill, it->origin);
+
+    while (fill->count)
+        image_close(&fill->media[--fill->count].image);
+    return error;
+}
+
+/* Fails if the original runs, and with -ESTALE if it has run since. */
+static int
+check_unchanged(struct fill *fill, const struct baseline_origin *origin)
+{
+    int error = fill_prepare(fill);
+    if (error)
+        return error;
+    return origin->disks == fill_chains_sum(fill) ? 0 : -ESTALE;
+}
+
+/* As fill_compare(), but a difference is -ESTALE if the original has run since. */
+static int
+compare(struct fill *fill, const struct baseline_origin *origin)
+{
+    int error = fill_compare(fill);
+    bool has_run = error == -EILSEQ && origin && origin->disks != fill_chains_sum(fill);
+    return has_run ? -ESTALE : error;
+}
+
+/* Returns whether an earlier cutover has published this machine, and has not confirmed it. */
+static bool
+find_cutover(const struct import *import, const json_t *machine, const char *name,
+             char ret_folder[PATH_MAX], struct baseline_origin *ret_origin)
+{
+    char baseline[PATH_MAX];
     if (!import->is_cutover || import->dry_run || import->job->hooks)
         return false;
-    if (!find_baseline(import, name, folder, path) || warm_exists(import->volume, name))
+    if (!find_baseline(import, name, ret_folder, baseline) || warm_exists(import->volume, name))
         return false;
+    return baseline_read(ret_folder, ret_origin) && ret_origin->machine == identity_sum(machine);
+}
 
+/* Reports such a guest, for its start and its comparison.  Once it has run, only a person starts
+ * it. */
+static int
+continue_cutover(struct import *import, const struct examination *it)
+{
+    struct why *why = &import->job->why;
+    const char *name = it->name;
+    bool stays_off = it->origin->stays_off;
+    int is_fresh = baseline_is_fresh(import->job->args.socket, name, why);
+    if (is_fresh < 0)
+        return is_fresh;
+
+    int error = is_fresh ? with_media(import, it, check_unchanged) : 0;
+    if (error == -ESTALE || error == -EILSEQ)
+        return WHY(why, BOT_EREFUSED,
+                   "%s was imported and has never run here, but its original has changed since: "
+                   "delete it here, and import it again",
+                   name);
+    if (error)
+        return datastore_explain(&import->source.datastore, error, why);
+
+    char path[PATH_MAX];
     struct conf *conf = NULL;
     struct conf_error unused;
-    if (conf_read(paths_join(folder, GUEST_CONF_NAME, path), &conf, &unused))
-        return false;
+    if (conf_read(paths_join(it->folder, GUEST_CONF_NAME, path), &conf, &unused))
+        return WHY(why, BOT_ECONFIG, "%s cannot be read; see botella show %s", path, name);
 
-    json_t *entry = json_pack("{s:s, s:s, s:[], s:[], s:b}", "name", name, "uuid",
-                              conf_text(conf, "uuid", ""), "disks", "notes", "started", false);
+    json_t *entry = json_pack("{s:s, s:s, s:[], s:[]}", "name", name, "uuid",
+                              conf_text(conf, "uuid", ""), "disks", "notes");
     conf_free(conf);
-    machine_note(entry, "an earlier run has imported it; this one only compares it");
+    if (!is_fresh || stays_off)
+        member_set_flag(entry, "started", false);
+    if (is_fresh && stays_off)
+        why_set(&import->unconverted,
+                "%s was imported unchanged, without virtio, and was not started", name);
+    machine_note(entry, "an earlier run has imported it");
     json_array_append_new(import->imported, entry);
-    return true;
+    return 0;
+}
+
+static int
+import_or_continue(struct import *import, json_t *machine)
+{
+    char own[GUEST_NAME_SIZE], folder[PATH_MAX];
+    const char *name = name_for(import, machine, own);
+    struct baseline_origin origin;
+
+    if (find_cutover(import, machine, name, folder, &origin))
+        return continue_cutover(import, &(struct examination){ machine, name, folder, &origin });
+    return import_guest(import, machine);
 }
 
 /* With several guests, one that fails does not stop the others. */
@@ -604,7 +719,7 @@ import_chosen(struct import *import, json_t *result)
     json_t *machine;
     int last = 0;
     json_array_foreach(import->chosen, i, machine) {
-        int error = continue_cutover(import, machine) ? 0 : import_guest(import, machine);
+        int error = import_or_continue(import, machine);
         if (error && (count == 1 || import->is_unreadable))
             return error;
         if (error) {
@@ -667,41 +782,17 @@ import_source(struct import *import, json_t *result)
     return error ? error : import_chosen(import, result);
 }
 
-/* As fill_compare(), for one guest of the open source. */
-static int
-compare_guest(const struct import *import, json_t *machine, const char *name, const char *folder)
-{
-    CLEANUP_FREE struct guest *guest = calloc(1, sizeof *guest);
-    if (!guest)
-        return WHY(&import->job->why, -ENOMEM, "out of memory");
-    if (json_array_size(json_object_get(machine, "disks")) > GUEST_DISKS_MAX)
-        return -EILSEQ;
-
-    struct fill *fill = &guest->fill;
-    fill->job = import->job;
-    fill->source = &import->source;
-    fill->machine = machine;
-    text_copy(fill->name, name);
-    text_copy(fill->folder, folder);
-
-    int error = open_media(import, guest);
-    if (!error)
-        error = fill_compare(fill);
-
-    while (fill->count)
-        image_close(&fill->media[--fill->count].image);
-    return error;
-}
-
 int
 import_compare(struct job *job, const char *folder)
 {
     struct import import = { .job = job };
 
     int error = source_open(job, &import.source);
-    if (!error)
-        error = compare_guest(&import, json_array_get(import.source.guests, 0), job->args.name,
-                              folder);
+    if (!error) {
+        json_t *machine = json_array_get(import.source.guests, 0);
+        error = with_media(&import, &(struct examination){ machine, job->args.name, folder },
+                           compare);
+    }
     source_close(&import.source);
     return error;
 }
@@ -721,11 +812,19 @@ confirm_guest(const struct import *import, json_t *machine, json_t *report)
                    "moved, or has lost its snapshot " BASELINE_SNAPSHOT,
                    name);
 
-    int error = compare_guest(import, machine, name, baseline);
+    struct baseline_origin origin;
+    bool has_origin = baseline_read(folder, &origin);
+    const struct examination it = { machine, name, baseline, has_origin ? &origin : NULL };
+    int error = with_media(import, &it, compare);
+    if (error == -ESTALE)
+        return WHY(why, error,
+                   "%s was imported, but its original has changed since, so nothing can be "
+                   "compared: check its data inside it, and delete its snapshot " BASELINE_SNAPSHOT,
+                   name);
     if (error == -EILSEQ)
         return WHY(why, BOT_ECORRUPT,
-                   "%s differs from its source, and may be running on wrong data: stop and delete "
-                   "it, and import it without --cutover",
+                   "%s differs from its source, and may be running on wrong data: stop it, and "
+                   "import the original under another --name, without --cutover",
                    name);
     if (error)
         error = datastore_explain(&import->source.datastore, error, why);

@@ -8,6 +8,7 @@
 #include "base/scope.h"
 #include "base/text.h"
 #include "hypervisor/conf/guest_conf.h"
+#include "import/baseline.h"
 #include "import/paths.h"
 
 #include <string.h>
@@ -119,19 +120,11 @@ find_copy(const struct remote *remote, json_t **ret_guest)
 static int
 is_fresh(const struct remote *remote)
 {
-    json_auto_t *described = NULL;
-
     int error = is_in_place(remote);
     if (error <= 0)
         return error;
-    error = job_call(remote->batch->args.import.socket, "guest.describe",
-                     json_pack("{s:s}", "name", remote->journal.name), &described,
-                     remote->batch->client.why);
-    if (error)
-        return error;
-
-    const json_t *record = json_object_get(described, "record");
-    return !record || json_says(record, "wanted", "nothing");
+    return baseline_is_fresh(remote->batch->args.import.socket, remote->journal.name,
+                             remote->batch->client.why);
 }
 
 int

@@ -233,6 +233,40 @@ case_compared_after_the_start() {
     expect 0 "" a delete a --yes
 }
 
+# interrupted_at_the_start: the guest is published, and has not run.
+interrupted_at_the_start() {
+    running SESPARSE
+    copies 0 1 $a --warm
+    esxi_power_off
+    halt_at a guest.wish a import $a --cutover
+    kill_hard a
+    start_daemon a
+    wait "$rig_held" || :
+}
+
+case_repeated() {
+    interrupted_at_the_start
+    imports '.verified and .started' $a --cutover
+    check runs_on a a
+    expect 0 "" a stop a
+    expect 0 "" a delete a --yes
+
+    echo "# neither another machine nor an original that has run makes the copy wrong"
+    interrupted_at_the_start
+    cp -p $a original.vmx
+    sed -i /^uuid.bios/d $a
+    echo 'uuid.bios = "56 4d 11 22 33 44 55 66-77 88 99 aa bb cc dd ee"' >>$a
+    expect 1 "there is a guest a" a import $a --cutover
+    cp -p original.vmx $a
+    perl "$esxi_tools/make-delta.pl" SESPARSE tree/a/a-1-delta.vmdk seen.raw 7 300000
+    expect 3 "its original has changed since" a import $a --cutover
+    check state_is a a stopped
+    expect 0 "" a start a
+    expect 1 "nothing can be compared" a import $a --cutover
+    expect 0 "" a stop a
+    expect 0 "" a delete a --yes
+}
+
 # The second disk has the snapshots of VMware Workstation, which qemu-img applies.
 case_interrupted() {
     running SESPARSE
