@@ -82,6 +82,12 @@ guest_lease(struct guest *guest, uint64_t until_ms)
         guest_feed(guest, GUEST_EV_VOLUME_SUSPENDED);
 }
 
+bool
+guest_lacks_only_lease(const struct guest *guest)
+{
+    return guest->lacks_lease && !guest->awaits_volume;
+}
+
 void
 guest_ungate(struct guest *guest)
 {

@@ -313,11 +313,14 @@ guest_host_suspend(struct guest_host *host, bool (*is_suspended)(void *arg, cons
 {
     for (struct guest *guest = host->guests, *next; guest; guest = next) {
         next = guest->next;
-        bool suspended = guest->lacks_lease || is_suspended(arg, guest->volume);
+        bool suspended = is_suspended(arg, guest->volume);
         for (unsigned n = 0; guest->resolved && n < GUEST_DISKS_MAX && !suspended; n++) {
             const struct guest_disk *disk = &guest->resolved->conf.disks[n];
             suspended = disk->present && disk->volume[0] && is_suspended(arg, disk->volume);
         }
+        guest->awaits_volume = suspended;
+        guest->keeps_pause = guest->keeps_pause && guest->change[0];
+        suspended = suspended || guest->lacks_lease || guest->keeps_pause;
         if (suspended != guest->machine.suspended)
             guest_feed(guest, suspended ? GUEST_EV_VOLUME_SUSPENDED : GUEST_EV_VOLUME_RESUMED);
     }

@@ -102,6 +102,8 @@ struct guest {
     bool devices_changed;               /* QEMU may lack devices that 'resolved' has */
     bool is_checked;                    /* a change is finding that out */
     bool lacks_lease;                   /* see guest_lease() */
+    bool awaits_volume;                 /* one of its volumes is suspended */
+    bool keeps_pause;                   /* a lease that returns does not end it before 'change' is over */
     bool sleeps;                        /* it has suspended itself to RAM */
     bool has_refused_keys;              /* a live key of its guest.conf is not applied */
     bool clock_is_unread;               /* it may have set its clock while nobody listened */

@@ -19,6 +19,7 @@
 #include "hypervisor/change/change_priv.h"
 #include "hypervisor/conf/guest_time.h"
 #include "hypervisor/files/guest_memory.h"
+#include "hypervisor/guest_outage.h"
 #include "hypervisor/monitor/guest_agent.h"
 #include "hypervisor/monitor/guest_transfer.h"
 #include "hypervisor/qemu/qmp_migration.h"
@@ -237,7 +238,11 @@ check_step(struct change *change, void *resident)
     if (resident)
         *(uint64_t *)resident = guest_transfer_resident_bytes(guest);
 
-    unsigned barring = GUEST_PAUSED_SPACE | GUEST_PAUSED_ERROR | GUEST_PAUSED_STORAGE;
+    /* The end of a lease pauses it like an outage, but no request has failed. */
+    guest->keeps_pause |= guest_lacks_only_lease(guest);
+    unsigned barring = GUEST_PAUSED_SPACE | GUEST_PAUSED_ERROR;
+    if (!guest->keeps_pause || guest->awaits_volume)
+        barring |= GUEST_PAUSED_STORAGE;
     if (resident)
         barring |= GUEST_PAUSED_OTHER;
     if (reasons & barring)
@@ -292,14 +297,15 @@ send_step(struct change *change, void *arg)
     return error ? gone(change) : CHANGE_LATER;
 }
 
-/* Returns -EALREADY if an administrator has paused it. */
+/* Returns -EALREADY if an administrator, an outage or the end of its lease keeps it paused. */
 static int
 is_held_step(struct change *change, void *is_saved)
 {
     struct guest *guest = change_guest(change);
     if (!guest)
         return BOT_ENOTRUNNING;
-    if (!(guest->machine.paused_by & GUEST_PAUSED_ADMIN))
+    unsigned holding = GUEST_PAUSED_ADMIN | (guest->machine.suspended ? GUEST_PAUSED_STORAGE : 0);
+    if (!(guest->machine.paused_by & holding))
         return 0;
 
     guest->machine.asleep = *(const bool *)is_saved;

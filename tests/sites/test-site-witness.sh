@@ -190,6 +190,29 @@ case_killed_failover() {
     settle
 }
 
+# A power failure takes the links before the hosts.
+case_suspended_without_a_lease() {
+    cut_links a-b a-w
+    wait_until is_paused a other
+    expect 0 "" a snapshot create other awake --memory
+    holds_for 2 is_paused a other
+    check is_paused a other
+    mend_links a-b a-w
+    settle
+
+    cut_links a-b a-w
+    wait_until is_paused a other
+    expect 0 "" a host drain --json
+    result '.suspended | tostring | contains("other")'
+    result '.power_cut | length == 0'
+    mend_links a-b a-w
+    check a host undrain
+    wait_until runs_on a other
+    check grep "guest other: its saved memory is loaded" a.log
+    wait_until runs_on a plain
+    settle
+}
+
 case_without_it_again() {
     expect 0 "" b site set east witness=
     wait_until is_unbound
