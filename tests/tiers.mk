@@ -52,7 +52,7 @@ LONG_TESTS += $(filter-out tests/lab/test-demo-quick.sh tests/model-based/test-f
 	$(call scripts,qualify,qualify) \
 	$(call scripts,sites,clock-jumps demo-sites full-and-old full-verbs site-checks \
 		site-failover site-faults site-groups site-handover site-return site-space \
-		site-volumes site-changed site-silence site-witness) \
+		site-volumes site-changed site-silence site-witness site-isolated) \
 	$(call scripts,snapshots,memory-faults) \
 	$(call scripts,storage,late-write mkfs-race volumes) \
 	$(call scripts,templates,concurrent create deploy-faults rules) \

@@ -14,6 +14,7 @@
 #include "daemon/zones/zones.h"
 #include "hypervisor/conf/guest_drill.h"
 #include "hypervisor/files/guest_memory.h"
+#include "hypervisor/guest_outage.h"
 #include "migrate/failover.h"
 
 #include <errno.h>
@@ -49,16 +50,24 @@ guest_of(const struct isolation *isolation, const struct stranded *it)
     return volume && strcmp(volume->uuid, it->volume) == 0 && !guest_is_down(guest) ? guest : NULL;
 }
 
+static struct uplink_count
+uplinks_of(struct guests *guests, const struct guest *guest)
+{
+    const struct volume *volume = guests_volume_of(guests, guest);
+    const struct qemu_config *running = guest_resolved(guest);
+    const struct guest_conf *conf = running ? &running->conf : guest_conf(guest);
+    return zones_count_uplinks(guests->agent, volume->zone, conf);
+}
+
 static bool
 is_unreachable(struct guests *guests, const struct guest *guest)
 {
-    const struct volume *volume = guests_volume_of(guests, guest);
-    if (!volume || guest_is_down(guest))
+    if (!guests_volume_of(guests, guest) || guest_is_down(guest))
         return false;
+    if (guest_lacks_only_lease(guest))
+        return true;
 
-    const struct qemu_config *running = guest_resolved(guest);
-    const struct guest_conf *conf = running ? &running->conf : guest_conf(guest);
-    const struct uplink_count uplinks = zones_count_uplinks(guests->agent, volume->zone, conf);
+    const struct uplink_count uplinks = uplinks_of(guests, guest);
     return uplinks.down && !uplinks.up;
 }
 
@@ -163,7 +172,10 @@ facts_of(const struct isolation *isolation, const struct stranded *it, const cha
     if (!guest)
         return facts;
 
-    bool runs = guest_machine(guest)->state == GUEST_RUNNING;
+    const struct guest_machine *machine = guest_machine(guest);
+    bool would_run = machine->state == GUEST_PAUSED && machine->paused_by == GUEST_PAUSED_STORAGE &&
+                     guest_lacks_only_lease(guest);
+    bool runs = machine->state == GUEST_RUNNING || would_run;
     facts.guest = runs ? ISOLATION_GUEST_RUNS : ISOLATION_GUEST_BUSY;
     facts.is_unreachable = is_unreachable(guests, guest);
     facts.may_leave = may_leave(guests, guest, entry);
@@ -251,11 +263,15 @@ static json_t *
 offer_of(const struct isolation *isolation, const struct stranded *it)
 {
     const struct guest *guest = guest_of(isolation, it);
-    json_auto_t *question = guest ? plan_question(isolation->guests->plan, guest, FIT_MIGRATE)
-                                  : NULL;
-    return json_pack("{s:O, s:O, s:I}", "conf", json_object_get(question, "conf"), "running",
+    if (!guest)
+        return NULL;
+
+    json_auto_t *question = plan_question(isolation->guests->plan, guest, FIT_MIGRATE);
+    const struct uplink_count uplinks = uplinks_of(isolation->guests, guest);
+    return json_pack("{s:O, s:O, s:I, s:b}", "conf", json_object_get(question, "conf"), "running",
                      json_object_get(question, "running"), "unreachable_ms",
-                     (json_int_t)(clock_now_ms() - it->state.unreachable_ms));
+                     (json_int_t)(clock_now_ms() - it->state.unreachable_ms), "has_uplinks",
+                     uplinks.up || uplinks.down);
 }
 
 static json_t *

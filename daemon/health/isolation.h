@@ -4,7 +4,7 @@
  * cluster network too.  isolation_step.h decides, and the hosts talk by letters.h:
  *
  *      isolated host                                    another host (taker.h)
- *      { asked_ms, offers: [{ conf, running, unreachable_ms }] } -->
+ *      { asked_ms, offers: [{ conf, running, unreachable_ms, has_uplinks }] } -->
  *                               <-- { accepts: { HOST: { asked_ms, guests: [NAME] } } }
  *      suspends the guest, and parks it on the taker (RUN_RECORD_PARKED)
  *      { leaving: [NAME] } -->                          failover resumes it

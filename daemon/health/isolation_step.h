@@ -27,14 +27,14 @@
 enum isolation_phase { ISOLATION_HERE, ISOLATION_OFFERED, ISOLATION_SAVING, ISOLATION_LEFT };
 
 enum isolation_guest {
-    ISOLATION_GUEST_RUNS,
+    ISOLATION_GUEST_RUNS, /* or would, if this host had the lease of a witness */
     ISOLATION_GUEST_BUSY, /* it is paused, or starts, ends or migrates */
     ISOLATION_GUEST_DOWN, /* on this host */
 };
 
 struct isolation_facts {
     enum isolation_guest guest;
-    bool is_unreachable; /* it has uplinks here, and all of them are down */
+    bool is_unreachable; /* all of its uplinks here are down, or its lease has ended */
     bool may_leave;      /* it can be suspended, and failover would resume it */
     bool others_leave;   /* the takers' answers do not allow for the guests that are on their way */
 

@@ -92,7 +92,7 @@ is_worth_examining(struct guests *guests, const struct volume *volume,
     uint64_t unreachable_ms = (uint64_t)json_number(offer, "unreachable_ms");
     char why[GUEST_WHY_SIZE];
 
-    if (!zones_count_uplinks(agent, volume->zone, conf).up)
+    if (json_flag(offer, "has_uplinks") && !zones_count_uplinks(agent, volume->zone, conf).up)
         return false;
     if (uplinks_spares_standby(agent, agent->host.name, unreachable_ms))
         return false;

@@ -28,7 +28,8 @@ site_scripts = tests/sites/test-sites.sh tests/sites/test-site-failover.sh \
 site_scripts += tests/sites/test-site-checks.sh tests/sites/test-full-and-old.sh
 site_scripts += tests/sites/test-maximums.sh tests/sites/test-clock-jumps.sh
 site_scripts += tests/sites/test-site-changed.sh
-site_scripts += tests/sites/test-site-silence.sh tests/sites/test-site-witness.sh
+site_scripts += tests/sites/test-site-silence.sh tests/sites/test-site-witness.sh \
+	tests/sites/test-site-isolated.sh
 SYSTEM_TESTS += $(site_scripts)
 dist_check_SCRIPTS += $(site_scripts)
 SYSTEM_TESTS += tests/sites/test-full-verbs.sh tests/sites/test-full-pool.sh
