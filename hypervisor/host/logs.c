@@ -152,10 +152,10 @@ logs_claim(const char *folder, json_t *links, const char *name, const char *uuid
     if (!*uuid || strcmp(get(&at, UUIDS, name, owner), id) == 0)
         return 0;
 
-    /* Logs without an owner go to this guest, unless it has its own or a zone. */
+    /* Logs without an owner go to this guest, unless it has its own. */
     bool known = locate(&at, id, stem);
     int error;
-    if (*owner || known || *zone) {
+    if (*owner || known) {
         error = set_aside(&at, name, *owner ? owner : name);
         if (error)
             return error;
@@ -189,10 +189,10 @@ logs_console_path(const char *folder, json_t *links, const char *name, const cha
     /* The name must not lead to another guest's log.  Without a UUID, 'id' is only "@ZONE" or "",
      * so only the owner's zone is compared. */
     bool by_uuid;
-    if (!owned)
-        by_uuid = *zone || (*uuid && known);
+    if (*uuid)
+        by_uuid = known || owned;
     else
-        by_uuid = *uuid || strcmp(strchrnul(owner, '@'), id) != 0;
+        by_uuid = owned && strcmp(strchrnul(owner, '@'), id) != 0;
 
     snprintf(to, size, "%s/%s.console.log", folder, by_uuid ? stem : name);
     return to;

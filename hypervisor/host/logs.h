@@ -8,7 +8,6 @@
  *
  * In a zone, UUID stands for UUID@ZONE.
  * Logs without an owner are from an older version, and go to the next guest of their name.
- * A guest in a zone does not get them, as they may be another zone's.
  */
 #ifndef BOTELLA_HYPERVISOR_HOST_LOGS_H
 #define BOTELLA_HYPERVISOR_HOST_LOGS_H

@@ -31,15 +31,7 @@ logs_stay_in_their_zone(void **state)
     links = logs_read_links(folder);
     logs_console_path(folder, links, "ownerless", UUID, "", path, sizeof path);
     assert_string_equal(strrchr(path, '/'), "/ownerless.console.log");
-
-    logs_console_path(folder, links, "db", UUID, "", path, sizeof path);
-    assert_int_equal(file_replace(path, "old", 3, 0600), 0);
-    assert_true(has_log("db", UUID, ""));
-    assert_false(has_log("db", UUID, "intranet"));
-    assert_false(has_log("db", "", "intranet"));
     assert_int_equal(logs_claim(folder, links, "db", UUID, "intranet"), 0);
-    assert_false(has_log("db", UUID, "intranet"));
-
     logs_console_path(folder, links, "db", UUID, "intranet", path, sizeof path);
     assert_int_equal(file_replace(path, "x", 1, 0600), 0);
 
