@@ -281,8 +281,8 @@ def rehearse(model: Model, dice: Dice, lab: Lab) -> None:
     reply.refused("the clone does not boot")
     reply.expect(["guests", {"guest": clone}, "started"], [True])
     machine = point.guest.machine
+    lab.botella(host, "stop", clone).exited(0)  # only its own host can read it while it runs
     check_folder(lab, host, f"/vmfs/{point.guest.volume}/vms/{clone}", machine)
-    lab.botella(host, "stop", clone).exited(0)
     lab.botella(host, "delete", clone, "--all", "--yes", "--purge").exited(0)
 
 
