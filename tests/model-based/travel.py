@@ -126,6 +126,16 @@ def rejoin(point: Machine, own: Machine, is_snapshot: bool = False) -> Machine:
     return machine
 
 
+def rename_file(guest: Guest, image: Image, file: str) -> None:
+    """Unlike a move, this also changes the definitions that the snapshots have saved."""
+    guest.relocate(image, Image(image.volume, file))
+    for snapshot in guest.snapshots.values():
+        if snapshot.saved_disks:
+            snapshot.saved_disks = {
+                number: Image(saved.volume, file) if saved.file == image.file else saved
+                for number, saved in snapshot.saved_disks.items()}
+
+
 def arrival(replica: Replica, point: SitePoint, name: str) -> Guest:
     """The guest that a point becomes: with the point's files, and those that never left."""
     guest, stay = replace(deepcopy(point.guest), name=name), deepcopy(replica.stay)
@@ -141,5 +151,5 @@ def arrival(replica: Replica, point: SitePoint, name: str) -> Guest:
             if image.file in {other.file for other in point.guest.machine.images}:
                 taken = {other.file for other in [*guest.machine.images, *guest.aside()]}
                 names = (f"disk{number}{f'-{n}' * (n > 1)}.img" for n in count(1))
-                guest.relocate(image, Image(image.volume, next(n for n in names if n not in taken)))
+                rename_file(guest, image, next(n for n in names if n not in taken))
     return guest
